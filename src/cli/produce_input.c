@@ -100,8 +100,8 @@ enum cli_exit cli_produce_input_next(struct cli_produce_input *input, struct cli
 static enum cli_exit format_take(struct cli_produce_input *input)
 {
     static const enum cli_flag csv_flags[] = {CLI_FLAG_SEPARATOR, CLI_FLAG_KEY_COLUMN,
-                                              CLI_FLAG_STRINGS,   CLI_FLAG_DECIMAL_MARK,
-                                              CLI_FLAG_AMOUNTS,   CLI_FLAG_ENCODING};
+                                              CLI_FLAG_STRINGS, CLI_FLAG_DECIMAL_MARK,
+                                              CLI_FLAG_AMOUNTS};
     struct cli *cli = input->cli;
     struct diag diag = {""};
     bool kcat = cli_flags_has(&cli->flags, CLI_FLAG_KCAT);
@@ -194,8 +194,8 @@ static enum cli_exit csv_read(struct cli_produce_input *input, const char *path)
                         separator);
     enum cli_exit result =
         cli_file_read(cli, input->file, path ? path : "stdin",
-                      cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &input->csv_text);
-    input->csv = (struct cli_csv){.text = text_slice(&input->csv_text),
+                      cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &input->whole);
+    input->csv = (struct cli_csv){.text = text_slice(&input->whole),
                                   .separator = *separator,
                                   .decimal_mark = *mark,
                                   .takes_amounts = cli_flags_has(&cli->flags, CLI_FLAG_AMOUNTS)};
@@ -251,6 +251,26 @@ static enum cli_exit csv_open(struct cli_produce_input *input, const char *path)
     return result;
 }
 
+/* Converts the whole input first, so that a wrong encoding writes no record. */
+static enum cli_exit file_convert(struct cli_produce_input *input, const char *path)
+{
+    struct cli *cli = input->cli;
+    if (!input->file)
+        return cli_fail(cli, CLI_USAGE, "name the file with -F FILE",
+                        "--encoding applies to a file or stdin, not to arguments");
+    enum cli_exit result =
+        cli_file_read(cli, input->file, path ? path : "stdin",
+                      cli_flags_text(&cli->flags, CLI_FLAG_ENCODING, ""), &input->whole);
+    if (result)
+        return result;
+    if (input->file != stdin)
+        (void)fclose(input->file);
+    input->file = fmemopen(input->whole.data, input->whole.size, "r");
+    if (!input->file)
+        cli_out_of_memory();
+    return CLI_OK;
+}
+
 enum cli_exit cli_produce_input_open(struct cli *cli, struct cli_produce_input *out)
 {
     const char *path = cli_flags_text(&cli->flags, CLI_FLAG_FILE, NULL);
@@ -259,6 +279,8 @@ enum cli_exit cli_produce_input_open(struct cli *cli, struct cli_produce_input *
     enum cli_exit result = format_take(out);
     if (!result && cli->argument_count == 1)
         result = file_open(out, path);
+    if (!result && !out->is_csv && cli_flags_has(&cli->flags, CLI_FLAG_ENCODING))
+        result = file_convert(out, path);
     if (!result)
         result = schemas_fetch(out);
     cli_template_input_init(&out->stream, out->file);
@@ -273,7 +295,7 @@ void cli_produce_input_close(struct cli_produce_input *input)
         (void)fclose(input->file);
     cli_template_input_deinit(&input->stream);
     cli_csv_close(&input->csv);
-    text_deinit(&input->csv_text);
+    text_deinit(&input->whole);
     text_deinit(&input->row);
     text_deinit(&input->schemas[0].bytes);
     text_deinit(&input->schemas[1].bytes);

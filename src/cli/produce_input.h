@@ -13,7 +13,7 @@ struct cli_produce_input {
     struct cli_template format;
     struct cli_template_input stream;
     bool is_csv;
-    struct text csv_text;
+    struct text whole; /* the input as UTF-8, if it is CSV or has a named encoding */
     struct cli_csv csv;
     size_t key_column; /* SIZE_MAX: none */
     struct text row;

@@ -106,6 +106,15 @@ class InputsTest(sql.SqlCase, command.CommandCase):
         self.assertIn("byte-order mark of UTF-8", done.err)
         self.csv("a\n", "--encoding", "none", code=command.USAGE)
 
+    def test_lines_in_other_code_pages(self):
+        for encoding in "cp1252", "utf-16":
+            for form, file in ("%v\\n", "Zoë\r\n€\r\n"), ("json", '{"value":"Zoë"}\n{"value":"€"}'):
+                done = self.leat_both("produce", "lines", "-f", form, "--report", "%v,",
+                                      "--encoding", encoding, stdin=file.encode(encoding))
+                self.assertEqual(done.out, "Zoë,€,")
+        self.leat_both("produce", "lines", "--encoding", "cp1252", stdin=b"")
+        self.leat_both("produce", "lines", "value", "--encoding", "cp1252", code=command.USAGE)
+
     def test_a_setting_that_names_another_server(self):
         self.leat("topic", "create", "kept")
         delete = ("topic", "delete", "kept", "--yes", "-X")

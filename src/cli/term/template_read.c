@@ -377,8 +377,7 @@ static enum err skip_mark(struct cli_template_input *input, struct diag *diag)
     if (start.size < 2 ||
         (memcmp(start.data, "\xff\xfe", 2) != 0 && memcmp(start.data, "\xfe\xff", 2) != 0))
         return ERR_OK;
-    diag_set(diag,
-             "the input is UTF-16: save it as UTF-8, or pipe it through iconv -f UTF-16 -t UTF-8");
+    diag_set(diag, "the input is UTF-16: save it as UTF-8, or add --encoding utf-16");
     return ERR_INVALID;
 }
 
