@@ -212,7 +212,6 @@ class DeniedSubjectsTest(jetstream.StreamCase):
                  (("out.*",), "", 20))
         for user, watch in (("g", "watch_g"), ("a", "watch_a"), ("a", "watch_b")):
             owner = self.owner(user)
-            owner.subscribe("out.*")
             for kind, (filters, queue, count) in itertools.product(("push", "pull"), cases):
                 if watch == "watch_b" and count == 0 and jetstream.IS_ORIGINAL:
                     continue  # nats-server checks the address of an imported delivery
@@ -220,7 +219,8 @@ class DeniedSubjectsTest(jetstream.StreamCase):
                         self.login(watch) as watcher:
                     sid = [watcher.subscribe(each, queue) for each in filters][-1]
                     watcher.settle()
-                    self.read(owner, kind, f"out.n{next(numbers)}", headers_only=bool(queue))
+                    owner.subscribe(out := f"out.n{next(numbers)}")
+                    self.read(owner, kind, out, headers_only=bool(queue))
                     self.assertEqual(self.count_denied(watcher, sid), count)
 
     def test_the_only_subscriber_is_checked_too(self):
