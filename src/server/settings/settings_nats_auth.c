@@ -44,6 +44,9 @@ static enum err read_rule(const struct server_field_walk *walk, const struct con
     struct slice text;
     if (!server_field_is_scalar(value))
         return conf_complain(walk->diag, &value->place, "a subject is expected");
+    if (value->type == CONF_BOOL) /* "deny: true" would deny only a subject of that name */
+        return conf_complain(walk->diag, &value->place,
+                             "a subject is expected: write \">\" for all, or quote this word");
     enum err err = server_field_read_text(walk, value, &text);
     if (err)
         return err;

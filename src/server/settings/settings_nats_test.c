@@ -231,6 +231,8 @@ static void test_users(void **state)
     server_settings_deinit(&fixture.settings);
     config = load_file(&fixture, "listen: none, authorization { users: [{user: a, permissions: {\n"
                                  "allow_responses: {max: -1, expires: \"-1s\"}}}] }");
+    assert_refused("authorization { users: [{user: a, permissions: {publish: {deny: true}}}] }",
+                   "a subject is expected");
     assert_int_equal(nats_config_user(config, SLICE_LITERAL("a"))->permissions->responses_max, -1);
     assert_int_equal(nats_config_user(config, SLICE_LITERAL("a"))->permissions->response_ttl_ms,
                      -1);
