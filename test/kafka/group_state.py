@@ -215,13 +215,14 @@ class HeartbeatTest(case.ServerCase):
         """Three members, one a client: (generation, member ids)."""
         members = []
         generation = 0
+        session_ms = 600_000  # No member sends heartbeats until all groups are founded.
         for newcomer in range(3):
             asked = []
-            clients[newcomer].send(JOIN_GROUP, 2, join_body(group, ""))
+            clients[newcomer].send(JOIN_GROUP, 2, join_body(group, "", session_ms))
             asked.append(newcomer)
             for number, member in enumerate(members):
                 self.await_call(clients[number], heartbeat_body(group, generation, member))
-                clients[number].send(JOIN_GROUP, 2, join_body(group, member))
+                clients[number].send(JOIN_GROUP, 2, join_body(group, member, session_ms))
                 asked.append(number)
             answers = {number: join_answer(clients[number].receive()[1]) for number in asked}
             self.assertEqual({code for code, *_ in answers.values()}, {0})

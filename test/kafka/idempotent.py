@@ -110,7 +110,10 @@ class LostAcknowledgementsTest(IdempotentCase):
         pause = threading.Event()
 
         def disturb():
-            for _ in range(30):
+            # A cut counts only if the producer has connected again since the previous one.
+            for number in range(1000):
+                if number >= 30 and self.proxy.cuts > 10:
+                    return
                 pause.wait(dice.uniform(0.02, 0.15))
                 self.proxy.swallow_answers()
                 pause.wait(dice.uniform(0, 0.05))

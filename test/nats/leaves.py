@@ -232,7 +232,7 @@ class Pair:
         token = account.token(user, "user", limits)
         claims = operator.token(account, "account", {"limits": {**limits, "conn": -1, "leaf": 1}})
         hub, spoke = self.sides()
-        # The files are saved as on Windows. nats-server refuses that for the operator's.
+        # Leat's files are saved as on Windows, which not every nats-server accepts.
         saved = {"encoding": "utf-8-sig", "newline": "\r\n"}
         (hub.folder / "operator.jwt").write_text(operator.token(operator, "operator", {}),
                                                  **(saved if hub.is_leat else {}))
@@ -241,7 +241,7 @@ class Pair:
         (spoke.folder / "site.creds").write_text(
             f"-----BEGIN NATS USER JWT-----\n{token}\n------END NATS USER JWT------\n\n"
             f"-----BEGIN USER NKEY SEED-----\n{user.seed}\n------END USER NKEY SEED------\n",
-            **saved)
+            **(saved if spoke.is_leat else {}))
         spoke.write(f"remotes: [{hub.remote(more='credentials: site.creds')}]").start()
         hub.wait_links(1)
         self.assertEqual(hub.links()[0]["account"], account.public)
