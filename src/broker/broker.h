@@ -254,7 +254,7 @@ struct broker_record_errors {
     size_t total;
     size_t count; /* entries in list; at most capacity */
     size_t capacity;
-    struct broker_record_error list[];
+    struct broker_record_error list[] COUNTED_BY(capacity);
 };
 void broker_append_error_text(const struct broker_record_error *fault, struct diag *out);
 
