@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "lib/base/map.h"
+#include "lib/base/text_utf8.h"
 
 /* Limits the work of validating default values, whose types may branch at every level. */
 #define DEFAULT_STEPS_MAX 1000000
@@ -567,7 +568,7 @@ static struct slice without_comments(struct arena *arena, struct slice text)
 static enum err text_parse(struct parser *parser, struct slice text, struct schemas_avro_type **out)
 {
     struct json_node *json;
-    text = without_comments(parser->arena, schemas_parsed_without_bom(text));
+    text = without_comments(parser->arena, text_utf8_skip_mark(text));
     enum err err =
         text.data ? json_parse(text, JSON_TREE_UNIQUE, parser->arena, &json) : ERR_NO_MEMORY;
     if (err == ERR_INVALID)

@@ -3,6 +3,7 @@
 #include "schema/schemas/jsonschema.h"
 
 #include "lib/base/percent.h"
+#include "lib/base/text_utf8.h"
 #include "schema/schemas/jsonschema_ids.h"
 
 #define NODE struct schemas_jsonschema_node
@@ -462,7 +463,7 @@ enum err schemas_jsonschema_parse(const struct schemas_source *source, bool is_l
         parser.import_count++;
     }
     if (!err)
-        err = json_parse(schemas_parsed_without_bom(source->text), JSON_TREE_UNIQUE, arena,
+        err = json_parse(text_utf8_skip_mark(source->text), JSON_TREE_UNIQUE, arena,
                          &parser.document);
     if (err == ERR_INVALID)
         return refuse(&parser, "the schema is not valid JSON, or is nested too deeply", SLICE_NULL);

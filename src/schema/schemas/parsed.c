@@ -40,12 +40,6 @@ bool schemas_parsed_type_read(struct slice name, enum schemas_type *out)
     return false;
 }
 
-struct slice schemas_parsed_without_bom(struct slice text)
-{
-    bool has_mark = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0;
-    return has_mark ? slice_make(text.data + 3, text.size - 3) : text;
-}
-
 enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct slice name)
 {
     const char *place = strchr(message, '%');

@@ -51,9 +51,6 @@ const struct schemas_avro *schemas_parsed_avro(const struct schemas_parsed *pars
 const struct schemas_jsonschema *schemas_parsed_json(const struct schemas_parsed *parsed);
 const struct schemas_protobuf *schemas_parsed_protobuf(const struct schemas_parsed *parsed);
 
-/* Strips the byte order mark that some editors put at the start of a file. */
-struct slice schemas_parsed_without_bom(struct slice text);
-
 /* Sets `diag` to the message, with '%' replaced by the name, and returns ERR_INVALID. */
 enum err schemas_parsed_refuse(struct diag *diag, const char *message, struct slice name);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/base/base64.h"
+#include "lib/base/text_utf8.h"
 
 bool schemas_protobuf_is_entry(const struct schemas_protobuf_block *block)
 {
@@ -101,7 +102,7 @@ enum err schemas_protobuf_parse(const struct schemas_source *source, bool is_len
     enum err err = ERR_OK;
     if (!descriptor_parse(source, arena, &file)) {
         file = (struct schemas_protobuf){0};
-        err = schemas_protobuf_read(schemas_parsed_without_bom(source->text), arena, &file, diag);
+        err = schemas_protobuf_read(text_utf8_skip_mark(source->text), arena, &file, diag);
     }
     if (!err)
         err = schemas_protobuf_resolve(&file, source, is_lenient, arena, diag);
