@@ -23,10 +23,12 @@ ISSUER = nkey.Key("A", 1)
 
 class OnCluster(bindings.Case):
     users = bindings.USERS
+    placement = None
 
     @classmethod
     def start(cls):
         cls.cluster = trio.Trio(
+            cores=3 if cls.placement else None, placement=cls.placement,
             config=f"{cls.users}\nkafka {{ anonymous: true, {bindings.KAFKA_USERS} }}",
             settings=f"authorizer.class.name={bindings.AUTHORIZER}\nleat.audit.log=true\n"
                      "super.users=User:ANONYMOUS;User:admin;User:boss\n"
@@ -55,6 +57,12 @@ class SubscribableTest(OnCluster, binding_rights.SubscribableTest):
 
 class GrantsTest(OnCluster, grants.GrantsTest):
     pass
+
+
+class SpreadGrantsTest(GrantsTest):
+    """The routes are away from core 0, as under load."""
+
+    placement = "spread"
 
 
 class JoiningTest(unittest.TestCase):

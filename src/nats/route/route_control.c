@@ -7,14 +7,18 @@
 // then costs one pause for each read, and a change that applies early is only one that is no longer
 // out of date.
 #include "lib/base/shrinkable.h"
+#include "nats/delivery/permit.h"
 #include "nats/route/route.h"
 
 #define GATHERED_SIZE_MAX SHRINKABLE("nats: gathered control frames", 32768, 1)
 
+/* The frames of permits have no endpoint on core 0. The route's core handles them like messages. */
 static bool is_addressed(const struct wire_nats_route_frame *frame)
 {
     return frame->op == WIRE_NATS_ROUTE_EXTENDED && frame->extension.endpoint.data &&
-           !(frame->extension.flags & WIRE_NATS_ROUTE_ANSWER);
+           !(frame->extension.flags & WIRE_NATS_ROUTE_ANSWER) &&
+           !slice_equal_text(frame->extension.endpoint, NATS_PERMIT_REQUEST) &&
+           !slice_equal_text(frame->extension.endpoint, NATS_PERMIT_GRANT);
 }
 
 /* --- core 0 ----------------------------------------------------------------------------------- */
