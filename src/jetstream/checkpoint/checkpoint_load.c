@@ -45,7 +45,10 @@ int64_t jetstream_checkpoint_install(struct jetstream_checkpoint *checkpoint)
     jetstream_index_delta_start(stream->index);
     file->is_chained = true;
     checkpoint->has_first_mapping = !file->is_encrypted;
-    checkpoint->seq = stream->next_seq = seq;
+    checkpoint->seq = seq;
+    /* The trim below can move the index beyond the checkpoint. A replica whose log has restarted
+     * inside a batch later gets that whole batch, and must not index its first messages. */
+    stream->next_seq = MAX(seq, (uint64_t)stream->hook_set.start + 1);
     checkpoint->must_write_all_ttls = false;
     if ((uint64_t)stream->hook_set.start + 1 > state.first_seq)
         (void)jetstream_limits_trim(stream, (uint64_t)stream->hook_set.start + 1);
