@@ -69,7 +69,7 @@ class FilesTest(Case):
     def test_dockerfile_installs_what_dev_installs(self):
         script = ('. tools/dev/packages.sh; need_command() { echo "$2"; }; '
                   'need_header() { echo "$2"; }; need_toolchains() { :; }; need_for_leat')
-        stage = (ROOT / "Dockerfile").read_text().split("\nFROM ")[1]
+        stage = (ROOT / "Dockerfile").read_text().split(" AS build\n")[1].split("\nFROM ")[0]
         self.assertEqual(set(run("sh", "-c", script, cwd=ROOT).split()) - set(stage.split()), set())
 
     def test_compose_files(self):
