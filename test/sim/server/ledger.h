@@ -43,6 +43,7 @@ struct writer {
     bool is_ordered; /* the log has its messages in the order in which they were first sent */
     uint8_t qos;     /* of an MQTT client whose messages reach the sessions; otherwise 0 */
     bool is_retained;
+    bool is_awaited;        /* a subscriber needs one more of its messages, so it does not rest */
     unsigned pending_count; /* messages that it will send again */
     uint64_t served_at;     /* sent_at of its latest acknowledged message */
 };

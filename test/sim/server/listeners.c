@@ -42,10 +42,11 @@ static void start(struct sim *sim)
 
 static const char *lack(struct sim *sim, uint64_t since)
 {
+    writer->is_awaited = false;
     for (size_t i = 0; i < COUNT_OF(listeners); i++)
-        if (listeners[i].served_at <= since)
-            return "an MQTT subscriber gets no messages, and is not told to leave";
-    return NULL;
+        writer->is_awaited |= listeners[i].served_at <= since;
+    return writer->is_awaited ? "an MQTT subscriber gets no messages, and is not told to leave"
+                              : NULL;
 }
 
 const struct workload listeners_workload = {"listeners", 8, .start = start, .lack = lack};

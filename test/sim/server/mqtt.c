@@ -59,7 +59,8 @@ static bool publisher_act(struct peer *peer)
     struct sim *sim = peer->sim;
     if (!publisher->client.is_ready)
         return true;
-    bool rests = sim->is_ending || sim_writer_rests(sim, publisher->writer.served_at);
+    uint64_t served_at = publisher->writer.is_awaited ? 0 : publisher->writer.served_at;
+    bool rests = sim->is_ending || sim_writer_rests(sim, served_at);
     while (publisher->flight_count < WINDOW && !rests && sim_dice(sim, 3) > 0) {
         struct flight flight = {ledger_new(&sim->ledger, &publisher->writer), 1};
         while (flight_find(publisher, flight.packet_id))
