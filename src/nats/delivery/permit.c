@@ -25,7 +25,7 @@ struct query {
     struct nats_message message; /* without a payload; peer is the consumer's node, or 0 */
     struct slice queue;
     struct slice filter; /* that a subscription must have; empty: any */
-    uint64_t core; /* of the consumer */
+    uint64_t core;       /* of the consumer */
     uint64_t id;
 };
 
