@@ -76,10 +76,10 @@ class ClusterTest(WithCluster):
         self.assertEqual(sorted(map(int, out.split())), list(range(100)))
         out = tool("consumer.group.ConsumerGroupCommand", "--describe", "--group", topic)
         self.assertEqual(len(re.findall(rf"^{topic} .* 0 +-", out, re.MULTILINE)), 4, out)
-        out = tool("kafka.admin.ConfigCommand", "--alter", "--entity-type", "topics",
+        out = tool("ConfigCommand", "--alter", "--entity-type", "topics",
                    "--entity-name", topic, "--add-config", "retention.ms=7777")
         self.assertIn("Completed", out)
-        out = tool("kafka.admin.ConfigCommand", "--describe", "--entity-type", "topics",
+        out = tool("ConfigCommand", "--describe", "--entity-type", "topics",
                    "--entity-name", topic)
         self.assertIn("retention.ms=7777", out)
 
@@ -127,6 +127,10 @@ class ClusterTest(WithCluster):
         self.work_through(member, "live")
         self.assertEqual(member.stop(), 0, member.tail())
         self.assertIsNotNone(case.eventually(lambda: 8 not in self.endpoints(), 20))
+
+
+class CopyTest(WithCluster):
+    assigns_to_cordoned = True
 
     def test_copies(self):
         """The replicas stay byte-identical, whichever node is killed."""
@@ -200,6 +204,8 @@ class Load:
 
 class InSyncTest(WithCluster):
     """The member hosts partitions like any other broker."""
+
+    assigns_to_cordoned = True
 
     def read(self, topic, port, *more):
         out = self.kafka.tool("consumer.ConsoleConsumer", "--topic", topic, "--partition", "0",
@@ -351,6 +357,7 @@ class CoordinatorTest(WithCluster):
 
 
 class SecureTest(WithCluster):
+    assigns_to_cordoned = True
     is_secure = True
 
     def test_nodes_that_ask_for_certificates(self):
@@ -365,6 +372,7 @@ class SecureTest(WithCluster):
 
 
 class LoginTest(WithCluster):
+    assigns_to_cordoned = True
     is_secure = True
     settings = logins("admin", "a", "admin", "leat", "ANONYMOUS")
 

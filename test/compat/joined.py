@@ -46,7 +46,7 @@ class JoinedTest(WithCluster):
         found = java.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
         coordinator = {1: java, 7: ours}[found["coordinators"][0]["node_id"]]
         self.assertEqual(loner.committed(coordinator), (3, "so far"))
-        out = self.kafka.tool("kafka.admin.ConfigCommand", "--describe", "--topic", "orders")
+        out = self.kafka.tool("ConfigCommand", "--describe", "--topic", "orders")
         self.assertIn(f"retention.ms={loner.RETENTION_MS}", out)
 
         # Kafka's broker has loaded the replicated batches and accepts the cluster's producers.

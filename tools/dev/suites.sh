@@ -138,6 +138,11 @@ run_cluster_test() {
         export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/6fe51a9c/build/leatd}"
         ;;
     esac
+    case " $* " in *" cluster"*)
+        KAFKA_43_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
+        export KAFKA_43_JARS
+        ;;
+    esac
     case " $* " in *" finalized"*)
         build_release 1ba827e1
         LEAT_04_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")

@@ -54,7 +54,8 @@ class Kafka:
     """The cluster's nodes and tools. With is_secure, nodes authenticate each other with
     certificates, or with the settings in `more` if given, and tools have their own listener."""
 
-    def __init__(self, folder, is_secure=False, more=""):
+    def __init__(self, folder, is_secure=False, more="", jars=JARS):
+        self.server_java = (*JAVA[:-1], jars + "/*")
         self.folder = pathlib.Path(folder)
         self.ports = {name: leatd.free_port() for name in ("controller", "internal", "broker")}
         if is_secure and not more:
@@ -69,8 +70,10 @@ class Kafka:
                 text += (f"listeners=INTERNAL://127.0.0.1:{self.ports['internal']},"
                          f"CLIENT://127.0.0.1:{self.ports['broker']}\n")
             path.write_text(text, encoding="ascii")
-            self.java("kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", str(path),
-                      *(["--standalone"] if name == "controller" else []))
+            subprocess.run([*self.server_java, "kafka.tools.StorageTool", "format", "-t",
+                            cluster_id, "-c", path,
+                            *(["--standalone"] if name == "controller" else [])],
+                           capture_output=True, timeout=START_S, check=True)
         self.cluster_id = cluster_id
 
     @staticmethod
@@ -90,8 +93,8 @@ class Kafka:
     def start(self, name):
         with open(self.folder / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(
-                [*JAVA, "kafka.Kafka", str(self.folder / f"{name}.properties")], stdout=log,
-                stderr=log)
+                [*self.server_java, "kafka.Kafka", str(self.folder / f"{name}.properties")],
+                stdout=log, stderr=log)
 
     def stop(self, name, number=15):
         process = self.processes.pop(name)
@@ -106,12 +109,14 @@ class Kafka:
 class WithCluster(unittest.TestCase):
     is_secure = False
     settings = ""
+    assigns_to_cordoned = False  # Kafka 4.4 refuses that, so the Java nodes then run 4.3.
 
     @classmethod
     def setUpClass(cls):
         work = tempfile.TemporaryDirectory(prefix="leat-cluster-")
         cls.addClassCleanup(work.cleanup)
-        cls.kafka = Kafka(work.name, cls.is_secure, cls.settings)
+        jars = os.environ["KAFKA_43_JARS"] if cls.assigns_to_cordoned else JARS
+        cls.kafka = Kafka(work.name, cls.is_secure, cls.settings, jars)
         cls.addClassCleanup(cls.kafka.close)
         cls.kafka.start("controller")
         cls.kafka.start("broker")
