@@ -54,6 +54,8 @@ class Kafka:
     """The cluster's nodes and tools. With is_secure, nodes authenticate each other with
     certificates, or with the settings in `more` if given, and tools have their own listener."""
 
+    server_java = JAVA
+
     def __init__(self, folder, is_secure=False, more="", jars=JARS):
         self.server_java = (*JAVA[:-1], jars + "/*")
         self.folder = pathlib.Path(folder)
