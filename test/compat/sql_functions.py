@@ -71,8 +71,11 @@ class Functions(sql.SqlCase):
     def test_text(self):
         rows = [(self.word(), self.word("a,ä", 2), self.dice.randint(-4, 9)) for _ in range(ROWS)]
         rows.append((None, "a", 1))
+        # An empty text has no characters, as in PostgreSQL. DuckDB finds an empty one.
+        parts = "CASE WHEN s || p = '' THEN [] ELSE split(s, p) END"
         self.compare("s, p, n", rows, (
-            "concat(s, p, n)", "concat_ws(p, s, NULL, n)", "split_part(s, p, n)", "split(s, p)",
+            "concat(s, p, n)", "concat_ws(p, s, NULL, n)", "split_part(s, p, n)",
+            ("split(s, p)", parts),
             "left(s, n)", "right(s, n)", "lpad(s, n, p || '.')", "rpad(s, n, p || '.')",
             "strpos(s, p)", "starts_with(s, p)", "ends_with(s, p)", "reverse(s)", "repeat(s, n)",
             "md5(s)", "sha1(s)", "sha256(s)", "char_length(s)", ("octet_length(s)", "strlen(s)"),
@@ -80,8 +83,8 @@ class Functions(sql.SqlCase):
             ("CAST(from_base64(to_base64(s)) AS TEXT)", "s"), "greatest(s, p)", "least(n, 3, NULL)",
             "if(n > 2, s, p)", "mod(n, 3)", ("split(s, ',')[abs(n)]", "split(s, ',')[abs(n)]"),
             ("split_index(s, ',', abs(n))", "split(s, ',')[abs(n) + 1]"),
-            ("cardinality(split(s, p))", "len(split(s, p))"), "array_contains(split(s, ','), p)",
-            "array_position(split(s, ''), p)",
+            ("cardinality(split(s, p))", f"len({parts})"), "array_contains(split(s, ','), p)",
+            ("array_position(split(s, ''), p)", "array_position(split(nullif(s, ''), ''), p)"),
             ("array_join(split(s, ','), p)", "replace(s, ',', p)")))
 
     def pattern(self, depth=2):
