@@ -28,13 +28,9 @@ class Load:
         self.producer = confluent_kafka.Producer({
             **CLIENT, "bootstrap.servers": servers, "client.id": "load", "acks": "all",
             "enable.idempotence": True, "max.in.flight": 1, "message.timeout.ms": 0,
-            "request.timeout.ms": 5000, "linger.ms": 5, "error_cb": self.failed})
+            "request.timeout.ms": 5000, "linger.ms": 5})
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
-
-    def failed(self, error):
-        if error.fatal():
-            self.errors.append(f"the producer gives up: {error}")
 
     def delivered(self, error, message, send):
         now_s = time.monotonic()
@@ -66,8 +62,9 @@ class Load:
                 self.sends.append(send)
             try:
                 self.producer.poll(0.01)
-            except confluent_kafka.KafkaException:
-                return  # failed() has recorded the error
+            except confluent_kafka.KafkaException as error:  # poll() raises a fatal error
+                self.errors.append(f"the producer gives up: {error}")
+                return
 
     def goes_on(self, timeout_s=60 * case.SLOWER):
         """Returns whether more records are acknowledged within the timeout, without an error."""
