@@ -125,9 +125,12 @@ static void metadata_fill(struct kafka_listing *listing)
     response->topics = broker_listing_alloc(data, count, sizeof(*response->topics));
     if (!response->brokers || !response->topics)
         return;
+    /* librdkafka forgets the brokers that a response omits, and never connects again after an empty
+     * list. So the fenced ones are listed while none is alive. */
+    bool lists_fenced = data->controller_id < 0;
     for (size_t i = 0; i < data->node_count; i++) {
         const struct broker_listing_node *node = &data->nodes[i];
-        if (broker_listing_is_alive(node))
+        if (lists_fenced ? node->host.data != nullptr : broker_listing_is_alive(node))
             response->brokers[response->brokers_count++] = (struct kafka_metadata_response_broker){
                 .node_id = node->id, .host = node->host, .port = node->port, .rack = node->rack};
     }

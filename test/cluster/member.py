@@ -71,13 +71,22 @@ class MemberTest(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def add_broker(self):
-        """Registers broker 1 as unfenced, with its client endpoint."""
+    def add_broker(self, fenced=False):
+        """Registers broker 1 with its client endpoint."""
         self.controller.add(controller.record(
             0, "register_broker", 4, broker_id=1, incarnation_id=b"\3" * 16, broker_epoch=1,
             end_points=[{"name": "INTERNAL", "host": "there", "port": 7001,
                          "security_protocol": 0}],
-            features=[], rack="r1", fenced=False, log_dirs=[b"\4" * 16]))
+            features=[], rack="r1", fenced=fenced, log_dirs=[b"\4" * 16]))
+
+    def test_lists_fenced_brokers_while_none_is_alive(self):
+        member = self.member()
+        self.wait_state(member, "fenced")
+        self.add_broker(fenced=True)
+        client = self.client(member)
+        case.eventually_equal(lambda: client.ask("Metadata", topics=None)["controller_id"], -1, 10)
+        brokers = client.ask("Metadata", topics=None)["brokers"]
+        self.assertLessEqual({1, 7}, {each["node_id"] for each in brokers})
 
     def test_answers_for_the_cluster(self):
         member = self.member()

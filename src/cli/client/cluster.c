@@ -63,7 +63,8 @@ static enum cli_exit learn(struct cli *cli, struct cli_cluster *cluster)
         return cli_fail(cli, CLI_UNREACHABLE, fix, "%s: %s", cluster->bootstrap_name, diag.text);
     cluster->id = response.cluster_id;
     cluster->controller = response.controller_id;
-    cluster->node_count = response.brokers_count;
+    /* A response without a controller lists only fenced brokers. */
+    cluster->node_count = response.controller_id < 0 ? 0 : response.brokers_count;
     cluster->nodes = cli_alloc(cli, MAX(cluster->node_count, 1), sizeof(*cluster->nodes));
     for (size_t i = 0; i < cluster->node_count; i++) {
         const struct kafka_metadata_response_broker *broker = &response.brokers[i];

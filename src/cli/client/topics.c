@@ -74,7 +74,7 @@ enum cli_exit cli_topics_require(struct cli *cli, const struct slice *names, siz
  * the response or a broker's setting rules the creation out. */
 static bool may_be_coming(struct cli *cli, const struct kafka_metadata_response *found)
 {
-    if (found->topics_count != 1 || found->brokers_count == 0 ||
+    if (found->topics_count != 1 || found->brokers_count == 0 || found->controller_id < 0 ||
         (found->topics->error_code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
          found->topics->error_code != KAFKA_LEADER_NOT_AVAILABLE))
         return false;
