@@ -13,6 +13,7 @@ from lib import api
 from lib import case
 from lib import leatd
 from lib.compat import load
+from lib.compat.cluster import CONFIG_TOOL
 from lib.compat.cluster import JAVA
 from lib.compat.cluster import SECURE
 from lib.compat.cluster import START_S
@@ -76,10 +77,10 @@ class ClusterTest(WithCluster):
         self.assertEqual(sorted(map(int, out.split())), list(range(100)))
         out = tool("consumer.group.ConsumerGroupCommand", "--describe", "--group", topic)
         self.assertEqual(len(re.findall(rf"^{topic} .* 0 +-", out, re.MULTILINE)), 4, out)
-        out = tool("ConfigCommand", "--alter", "--entity-type", "topics",
+        out = tool(CONFIG_TOOL, "--alter", "--entity-type", "topics",
                    "--entity-name", topic, "--add-config", "retention.ms=7777")
         self.assertIn("Completed", out)
-        out = tool("ConfigCommand", "--describe", "--entity-type", "topics",
+        out = tool(CONFIG_TOOL, "--describe", "--entity-type", "topics",
                    "--entity-name", topic)
         self.assertIn("retention.ms=7777", out)
 

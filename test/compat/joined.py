@@ -8,6 +8,7 @@ from lib import batch
 from lib import case
 from lib import command
 from lib.cluster import loner
+from lib.compat.cluster import CONFIG_TOOL
 from lib.compat.cluster import WithCluster
 
 
@@ -46,7 +47,7 @@ class JoinedTest(WithCluster):
         found = java.ask("FindCoordinator", 4, key_type=0, coordinator_keys=["g"])
         coordinator = {1: java, 7: ours}[found["coordinators"][0]["node_id"]]
         self.assertEqual(loner.committed(coordinator), (3, "so far"))
-        out = self.kafka.tool("ConfigCommand", "--describe", "--topic", "orders")
+        out = self.kafka.tool(CONFIG_TOOL, "--describe", "--topic", "orders")
         self.assertIn(f"retention.ms={loner.RETENTION_MS}", out)
 
         # Kafka's broker has loaded the replicated batches and accepts the cluster's producers.

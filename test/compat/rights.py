@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 import os
 import pathlib
-import re
 import shutil
 import signal
 import subprocess
@@ -13,6 +12,7 @@ from lib import case
 from lib import leatd
 from lib import nats
 from lib import nkey
+from lib.compat.cluster import CONFIG_TOOL
 from lib.compat.cluster import JAVA
 from lib.compat.cluster import TOOL_S
 from lib.nats_cases.program import Program
@@ -56,14 +56,12 @@ class KafkaTools(unittest.TestCase):
 
     def test_users_and_acls(self):
         users = ("--entity-type", "users", "--entity-name", "carol")
-        is_moved = not re.search(r"-4\.[0-3]\.\d+$", os.environ["KAFKA_JARS"])  # in Kafka 4.4
-        config = "ConfigCommand" if is_moved else "kafka.admin.ConfigCommand"
         self.assertIn("Created topic orders.", self.tool("TopicCommand", "--create", "--topic",
                                                          "orders"))
-        said = self.tool(config, "--alter", *users, "--add-config",
+        said = self.tool(CONFIG_TOOL, "--alter", *users, "--add-config",
                          "SCRAM-SHA-256=[iterations=8192,password=carolsecret]")
         self.assertIn("Completed updating config for user carol.", said)
-        said = self.tool(config, "--describe", *users)
+        said = self.tool(CONFIG_TOOL, "--describe", *users)
         self.assertIn("SCRAM-SHA-256=iterations=8192", said)
         self.assertNotIn("orders", self.tool("TopicCommand", "--list", user="carol"))
         self.assertIn("TopicAuthorizationException", self.produce())
@@ -82,7 +80,7 @@ class KafkaTools(unittest.TestCase):
         self.tool("AclCommand", "--add", "--producer", "--allow-principal", "User:carol",
                   "--topic", "orders")
         self.assertNotIn("Exception", self.produce())
-        self.tool(config, "--alter", *users, "--delete-config", "SCRAM-SHA-256")
+        self.tool(CONFIG_TOOL, "--alter", *users, "--delete-config", "SCRAM-SHA-256")
         self.assertIn("SaslAuthenticationException", self.produce())
 
 

@@ -138,7 +138,7 @@ run_cluster_test() {
         export LEAT_PREVIOUS="${LEAT_PREVIOUS:-$root/build/6fe51a9c/build/leatd}"
         ;;
     esac
-    case " $* " in *" cluster"*)
+    case " $* " in *" cluster"* | *" finalized"*)
         KAFKA_43_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
         export KAFKA_43_JARS
         ;;
@@ -147,7 +147,7 @@ run_cluster_test() {
         build_release 1ba827e1
         LEAT_04_JARS=$("$root/build/1ba827e1/tools/controller_jars" "$root/build/1ba827e1")
         KAFKA_NEXT_JARS=$KAFKA_JARS
-        KAFKA_JARS=$("$root/tools/kafka_jars" "$root/build/compat" 4.3.0)
+        KAFKA_JARS=$KAFKA_43_JARS
         export LEAT_04="$root/build/1ba827e1/build/leatd" LEAT_04_JARS KAFKA_NEXT_JARS
         ;;
     esac

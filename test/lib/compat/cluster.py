@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import unittest
@@ -16,6 +17,8 @@ from lib.cluster.member import Member
 
 JARS = os.environ["KAFKA_JARS"]
 JAVA = ("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", JARS + "/*")
+# Kafka 4.4 has moved this tool to the package of the others.
+CONFIG_TOOL = ("kafka.admin." if re.search(r"-4\.[0-3]\.\d+$", JARS) else "") + "ConfigCommand"
 START_S = 180 * case.SLOWER
 SESSION_S = 9 * 3 + 30
 
